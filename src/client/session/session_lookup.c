@@ -6,6 +6,7 @@
 #include "client/state.h"
 #include "kv_gateway.h"
 #include "model/causal/causal.h"
+#include "model/garbage/expired.h"
 
 #define PROOFS_MAX 4u
 
@@ -33,6 +34,7 @@ struct lookup {
     uint32_t proofs;     /* How often STEP_MEMBERS or STEP_CONFIRM has begun. */
     uint64_t passed_hlc; /* The token or an answer has shown that this time has passed. */
     bool has_majority;
+    bool has_holder; /* A replica has answered, or a coordinator has reported the key absent. */
     struct stamp majority_stamp;
     struct lookup_result result;
     size_t need_count;
@@ -153,11 +155,18 @@ static bool needs_confirmation(const struct client *c, const struct lookup *l)
            stamp_cmp(l->majority_stamp, l->result.row.stamp) != 0;
 }
 
+/* The search reads single nodes, so it must itself keep the coordinators' rule that an expiry needs a holder of the partition. */
+static bool is_expiry_in_doubt(const struct lookup *l)
+{
+    return !l->has_holder && !l->has_majority &&
+           row_may_have_expired(&l->result.row, l->result.hlc, EXPIRY_KEEP_MS);
+}
+
 /* Ends the lookup if the rows so far decide it. */
 static void conclude_if_met(struct client *c, uint64_t now_us, struct lookup *l)
 {
     bool settles = l->order.goal == LOOKUP_SETTLE;
-    if (needs_confirmation(c, l))
+    if (needs_confirmation(c, l) || is_expiry_in_doubt(l))
         return;
     if (meets_all(l, EVIDENCE_SO_FAR))
         conclude(c, now_us, l, settles && l->step != STEP_MAJORITY ? LOOKUP_TOO_OLD : LOOKUP_MET);
@@ -401,6 +410,7 @@ static bool take_row(struct client *c, struct lookup *l, const struct client_req
         l->result.guarded = r->causal.guarded;
     }
     take_time(l, r);
+    l->has_holder |= l->step == STEP_REPLICAS || (l->step != STEP_MEMBERS && status == KV_E_NOT_FOUND);
     if (is_majority_read(c, r)) {
         l->has_majority = true;
         l->majority_stamp = row->stamp;

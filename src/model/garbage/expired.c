@@ -1,6 +1,7 @@
 /* See expired.h. */
 #include "model/garbage/expired.h"
 
+#include "model/clock.h"
 #include "model/paged.h"
 
 uint64_t row_payload_expiry(const struct row *head)
@@ -26,4 +27,13 @@ struct row row_without_expired_payload(const struct row *row, uint64_t by_hlc)
     MUTANT(expiry_forgets_round, tombstone.flags = ROW_TOMBSTONE);
     MUTANT(expiry_empties_value, tombstone.flags ^= ROW_TOMBSTONE; tombstone.expires_hlc = row->expires_hlc);
     return tombstone;
+}
+
+bool row_may_have_expired(const struct row *visible, uint64_t hlc, uint32_t keep_ms)
+{
+    if (row_is_absent(visible))
+        return false;
+    /* The reader's clock may lag behind that of the node which has dropped the payload. */
+    return row_is_dead(visible, 0) ? hlc_is_older(visible->stamp.hlc, hlc, keep_ms / 2)
+                                   : row_is_dead(visible, hlc);
 }

@@ -13,6 +13,8 @@
 
 #include "model/row.h"
 
+#define EXPIRY_KEEP_MS 600000u /* How long an expired row keeps its payload by default. */
+
 /* When the payload of a row with this header expires, or 0 if the payload must stay. The header does not reveal a root. */
 uint64_t row_payload_expiry(const struct row *head);
 
@@ -24,5 +26,9 @@ static inline bool row_payload_has_expired(const struct row *head, uint64_t by_h
 
 /* The tombstone that replaces a whole row whose payload has expired by `by_hlc`. It is absent if the row must stay. */
 struct row row_without_expired_payload(const struct row *row, uint64_t by_hlc);
+
+/* Whether a visible row is dead at `hlc`, perhaps only because it has expired. Such a row says nothing about the renewals that its
+ * node was not sent. An old tombstone may have replaced an expired value, so only a recent one proves a delete. */
+bool row_may_have_expired(const struct row *visible, uint64_t hlc, uint32_t keep_ms);
 
 #endif

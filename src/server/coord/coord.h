@@ -24,7 +24,7 @@
  * Absent everywhere: all of the N are asked, until N-M+1 homes prove it. A home that is slow is waited for,
  * and the get is `timeout` when it says nothing in time; if homes cannot be reached, a sloppy answer comes
  * without proof (`proven` 0). It still needs a majority of the replicas, or one node that holds the partition, and is otherwise
- * "unavailable" with `no_holder`. An expired row needs the same, because other nodes may have a renewal. Apart from that, a
+ * "unavailable" with `no_holder`. A row that may have expired needs the same, because other nodes may have a renewal. Apart from that, a
  * tombstone or an expired row is a row that was found: not_found, and `proven` if R is a majority. isolation.h has the gets that
  * find the row of a round.
  *
@@ -79,6 +79,7 @@ struct coord;
 struct coord_config {
     uint32_t self;
     uint32_t value_max_bytes;
+    uint32_t keep_expired_ms; /* As in model/garbage/expired.h. */
     /* Takes over a get that finds an update's row at too few homes: whether that was decided, only
      * another round of updates can tell (server/coord/conditional/update.h). `m` asks for it. */
     void (*settle)(void *arg, const struct step *at, struct endpoint client, const struct message *m);

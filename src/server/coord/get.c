@@ -24,6 +24,7 @@
 #include "server/coord/internal.h"
 #include "model/guarded.h"
 #include "model/causal/flatten.h"
+#include "model/garbage/expired.h"
 #include "model/rank.h"
 
 #define MOVING_DISTANCE 64u /* beyond every distance that is measured */
@@ -240,13 +241,12 @@ static bool may_report_absence(const struct request *r)
            quorum_judge_majority(&r->quorum, &(struct votes){.yes = request_ok(r)}) == QUORUM_WON;
 }
 
-/* A tombstone records a delete, but an expired value says nothing about the renewals that its node was not sent. */
-static bool is_expiry_in_doubt(const struct request *r)
+static bool is_expiry_in_doubt(const struct coord *c, const struct request *r)
 {
     if (r->op != OP_GET || may_report_absence(r))
         return false;
     struct row visible = row_visible_header(&r->row, blob_bytes(r->row.payload));
-    return !row_is_dead(&visible, 0) && row_is_dead(&visible, r->began_hlc);
+    return row_may_have_expired(&visible, r->began_hlc, c->config.keep_expired_ms);
 }
 
 /* A read before a write accepts this answer, and needs an expired state as the context of that write. */
@@ -261,7 +261,7 @@ static void answer_row(struct coord *c, const struct step *t, struct request *r)
 {
     if (r->op == OP_GET)
         repair_stale(c, t, r);
-    if (is_expiry_in_doubt(r)) /* An answer that came during the write-back may have brought this row. */
+    if (is_expiry_in_doubt(c, r)) /* An answer that came during the write-back may have brought this row. */
         fail_without_holder(c, t, r);
     else
         get_answer(c, t, r);
@@ -527,7 +527,7 @@ static void judge(struct coord *c, const struct step *t, struct request *r)
             fail(c, t, r);
     } else if (another_may_answer(r, &votes, t->now.mono_us) && t->now.mono_us < r->deadline_us) {
         return;
-    } else if ((row_is_absent(&r->row) && r->op == OP_GET) || is_expiry_in_doubt(r)) {
+    } else if ((row_is_absent(&r->row) && r->op == OP_GET) || is_expiry_in_doubt(c, r)) {
         prove_absence(c, t, r);
     } else if (needs_round(c, r)) {
         hand_over(c, t, r);

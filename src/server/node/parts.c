@@ -72,6 +72,7 @@ static int create_coord(struct node *n)
 {
     struct coord_config config = {.self = n->self,
                                   .value_max_bytes = n->value_max_bytes,
+                                  .keep_expired_ms = n->expiry.keep_ms,
                                   .settle = settle,
                                   .ping = timing_ping,
                                   .stored = actors_stored,

@@ -97,6 +97,26 @@ static void payloads_expire_in_outage(struct run *r)
 SCENARIO(payloads_expire_in_outage, NODES,
          "values expire while a node is down, and only their versions stay");
 
+static void fallback_drops_payload(struct run *r)
+{
+    struct writer w = {.kv = sim_kv_create(sim_of(r))};
+    uint32_t at[PREFERENCE_MAX];
+    places_of(r, "k", at);
+    rest(r, 3000);
+    crash(r, at[0]);
+    expect(r, put_for(r, "k", "old", TTL_MS) == KV_OK, "a fallback node takes a lease");
+    rest(r, 100);
+    crash(r, at[1]);
+    crash(r, at[2]);
+    rest(r, DROPPED_MS);
+    expect(r, is_tombstone(r, at[3], "k"), "the fallback node has dropped the expired value");
+    writer_submit(&w, at[3], 0, (struct client_order){.op = CLIENT_GET, .key = bytes_str("k")});
+    expect(r, writer_await(r, &w) == KV_E_UNAVAILABLE, "its tombstone does not rule out a renewal");
+    sim_kv_destroy(w.kv);
+}
+SCENARIO(fallback_drops_payload, 7,
+         "all replicas of a key die, and a fallback node's expired copy becomes a tombstone");
+
 static void minority_runs_ahead(struct run *r)
 {
     struct writer w = {.kv = sim_kv_create(sim_of(r))};

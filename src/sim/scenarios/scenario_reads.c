@@ -1,4 +1,5 @@
 /* Scenarios of plain gets whose key has lost its replicas, is locked, or has an undecided row. */
+#include <stdio.h>
 #include <string.h>
 
 #include "client/session/session.h"
@@ -66,6 +67,50 @@ static void expiry_needs_holder(struct run *r)
            "a read before a write goes on");
 }
 SCENARIO(expiry_needs_holder, 5, "all replicas of a key die, and a fallback node has an expired copy");
+
+static int ask_alone(struct run *r, uint32_t node, struct client_order order, uint64_t ttl_ms)
+{
+    struct writer w = {.kv = sim_kv_create(sim_of(r)), .busy = true};
+    char via[16];
+    (void)snprintf(via, sizeof via, "n%u", node);
+    struct kv_request request = {.r = 1, .w = 1, .via = via, .ttl_ms = ttl_ms};
+    order.key = bytes_str("k");
+    order.request = &request;
+    order.callback.result = writer_on_result;
+    order.arg = &w;
+    KV_ASSERT(sim_kv_submit(w.kv, &order) == KV_OK);
+    int status = writer_await(r, &w);
+    sim_kv_destroy(w.kv);
+    return status;
+}
+
+static void session_finds_expired_copy(struct run *r)
+{
+    uint32_t at[PREFERENCE_MAX];
+    struct client_order write = {.op = CLIENT_PUT, .value = bytes_str("value")};
+    places_of(r, "k", at);
+    rest(r, 3000);
+    for (uint32_t place = 0; place < 3; place++)
+        crash(r, at[place]);
+    cut(r, at[3], at[4]);
+    rest(r, 10000);
+    expect(r, ask_alone(r, at[3], write, 0) == KV_OK, "one fallback node takes a value");
+    KV_ASSERT(session_open(bytes_str(KV_SESSION_NEW), &write.session) == KV_OK);
+    expect(r, ask_alone(r, at[4], write, 1000) == KV_OK, "the other takes a session's lease");
+    rest(r, 2000);
+    struct client_order read = {.op = CLIENT_GET, .session = write.session};
+    expect(r, ask_alone(r, at[3], read, 0) == KV_E_UNAVAILABLE,
+           "the expired lease does not rule out a renewal");
+    heal(r);
+    for (uint32_t place = 0; place < 3; place++)
+        start(r, at[place]);
+    rest(r, 10000);
+    expect(r, ask_alone(r, at[3], read, 0) == KV_E_NOT_FOUND, "the replicas report the expiry");
+    session_unref(write.session);
+    expect_put(r, "k", "last", true);
+}
+SCENARIO(session_finds_expired_copy, 5,
+         "a session searches for its version, and only a fallback node has it, expired");
 
 static void absence_after_refill(struct run *r)
 {

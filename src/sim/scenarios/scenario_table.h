@@ -119,6 +119,7 @@
     X(late_lock_after_commit)        \
     X(absence_needs_holder)          \
     X(expiry_needs_holder)           \
+    X(session_finds_expired_copy)    \
     X(absence_after_refill)          \
     X(absence_while_behind)          \
     X(get_meets_locks)               \
@@ -229,6 +230,7 @@
 #define SCENARIO_KEEP_EXPIRED_MS 3000u
 #define EXPIRY_SCENARIO_TABLE(X) \
     X(payloads_expire_in_outage) \
+    X(fallback_drops_payload)    \
     X(minority_runs_ahead)       \
     X(full_disk_stops_clock)     \
     X(renewal_meets_drop)        \

@@ -12,8 +12,7 @@
 
 #include "base/buf.h"
 #include "model/event.h"
-
-#define EXPIRY_KEEP_MS 600000u
+#include "model/garbage/expired.h"
 
 /* The values of the metric garbage_overdue. */
 enum garbage_cause { GARBAGE_NOT_OVERDUE, GARBAGE_MEMBER_DOWN, GARBAGE_RING_CHANGE, GARBAGE_ROUNDS_FAIL };

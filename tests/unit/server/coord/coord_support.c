@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "model/garbage/expired.h"
 
 #define START_MS UINT64_C(1700000000000)
 
@@ -56,8 +57,11 @@ static struct world *create(uint32_t members, uint32_t replicas, uint32_t positi
     w->next_id = 1000;
     w->self = self_id ? self_id : w->list[position];
     assert_int_equal(outbox_init(&w->out), KV_OK);
-    struct coord_config config = {
-        .self = w->self, .value_max_bytes = VALUE_MAX_BYTES, .relay = count_relayed, .settle_arg = w};
+    struct coord_config config = {.self = w->self,
+                                  .value_max_bytes = VALUE_MAX_BYTES,
+                                  .keep_expired_ms = EXPIRY_KEEP_MS,
+                                  .relay = count_relayed,
+                                  .settle_arg = w};
     assert_int_equal(coord_create(&config, &w->coord), KV_OK);
     coord_ring_set(w->coord, &(struct step){.now = w->now, .out = &w->out}, w->ring);
     for (uint32_t i = 0; i < members; i++)
