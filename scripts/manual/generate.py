@@ -12,6 +12,7 @@ import re
 import socket
 import subprocess
 import sys
+import textwrap
 import time
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
@@ -26,6 +27,8 @@ PAGES = ("options.md", "commands.md", "metrics.md")
 DIFFERENCES = Path(__file__).resolve().with_name("redis-differences.txt")
 MARKED = re.compile(r"(<!-- generated: (.+?) -->\n).*?(<!-- end -->)", re.DOTALL)
 STATISTIC = re.compile(r'X\((\w+), (COUNTER|GAUGE)\w*,[^"]*("(?:[^"\\]|\\.)*")\)')
+OPTION = re.compile(r"(?m)^( +(?:-\w, )?--\S+)(\s+).*\n(?: {20}.*\n)*")  # One option, with its description.
+OPTION_NAMES = re.compile(r"(?m)^ +\[--.*\n")  # In kvcli's overview, below each command.
 DEPRECATED_SUFFIX = "_support"  # Nodes still report these constants, but the manual omits them.
 START_S = 60
 # The help would otherwise follow the user's language and layout, and the servers the user's cluster.
@@ -41,10 +44,22 @@ def help_text(*command: str | Path) -> str:
     return f"```text\n{subprocess.check_output(command, env=ENVIRONMENT, text=True)}```\n"
 
 
+def without_repeats(text: str, command: str, described: dict[str, str]) -> str:
+    """Replaces a long description that an earlier command has too by that command's name, which `described` records."""
+    def shorten(option: re.Match[str]) -> str:
+        first = described.setdefault(option[0], command)
+        is_kept = first == command or option[0].count("\n") == 1
+        return option[0] if is_kept else f"{option[1]}{option[2]}See {first}.\n"
+
+    return OPTION.sub(shorten, text)
+
+
 def kvcli_commands(kvcli: Path) -> str:
     overview = subprocess.check_output([kvcli, "help"], env=ENVIRONMENT, text=True)
     names = re.findall(r"(?m)^[a-z]+", overview)
-    return "\n".join(f"### kvcli {name}\n\n{help_text(kvcli, 'help', name)}" for name in names)
+    described: dict[str, str] = {}
+    sections = {name: without_repeats(help_text(kvcli, "help", name), name, described) for name in names}
+    return "\n".join(f"### kvcli {name}\n\n{text}" for name, text in sections.items())
 
 
 def free_ports(count: int) -> list[int]:
@@ -103,19 +118,39 @@ def redis_differences() -> dict[str, list[str]]:
     return differences
 
 
+def command_group(title: str, differences: dict[str, str]) -> str:
+    """Lists all commands of the group. Those with the same difference share a row."""
+    names: dict[str, list[str]] = {}
+    for name, difference in differences.items():
+        names.setdefault(difference, []).append(f"`{name}`")
+    same = names.pop("", [])
+    parts = [f"## {title}\n"]
+    if same:
+        parts.append(textwrap.fill(f"As in Redis: {', '.join(same)}.", 120) + "\n")
+    if rows := [[", ".join(row), text] for text, row in names.items()]:
+        parts.append(table(["Commands", "Difference from Redis"], rows))
+    return "\n".join(parts)
+
+
 def redis_commands(port: int) -> str:
     with reply_to(port, "COMMAND DOCS\r\n") as reply:
         docs = read_resp(reply)
     differences = redis_differences()
-    groups: dict[str, list[list[str]]] = {}
+    groups: dict[str, dict[str, str]] = {}
     for name, pairs in zip(docs[::2], docs[1::2]):
         fields = dict(zip(pairs[::2], pairs[1::2]))
-        difference = " ".join(differences.pop(name.upper(), []))
-        groups.setdefault(fields["group"], []).append([f"`{name.upper()}`", fields["summary"], difference])
+        groups.setdefault(fields["group"], {})[name.upper()] = " ".join(differences.pop(name.upper(), []))
     if differences:
         raise RuntimeError(f"{DIFFERENCES.name} names {next(iter(differences))}, which is no command of the gateway")
-    heading = ["Command", "Summary", "Difference from Redis"]
-    return "\n".join(f"## {group}\n\n{table(heading, rows)}" for group, rows in sorted(groups.items()))
+    return "\n".join(command_group(title, commands) for title, commands in sorted(groups.items()))
+
+
+def tables_by_type(rows: Iterable[tuple[str, str, str]]) -> str:
+    """Each row has a metric's name, its type and its meaning."""
+    types: dict[str, list[list[str]]] = {}
+    for name, kind, meaning in rows:
+        types.setdefault(kind.capitalize(), []).append([f"`{name}`", meaning])
+    return "\n".join(table([kind, "Meaning"], metrics) for kind, metrics in sorted(types.items()))
 
 
 def series(port: int) -> str:
@@ -123,21 +158,23 @@ def series(port: int) -> str:
         found = re.findall(r"(?m)^# HELP (\w+) (.*)\n# TYPE \1 (\w+)", reply.read().decode())
     if not found:
         raise RuntimeError(f"port {port} exports no metrics")
-    return table(["Series", "Type", "Meaning"], ([f"`{name}`", kind, meaning] for name, meaning, kind in found))
+    return tables_by_type((name, kind, meaning) for name, meaning, kind in found)
 
 
 def statistics() -> dict[str, str]:
     """No single node reports all statistics, because some need a hub, TLS or several data centres."""
     header = (TOP / "src/model/stats.h").read_text().replace("\\\n", "")
     groups = {name: STATISTIC.findall(body) for name, body in re.findall(r"(?m)^#define (\w+)\(X\)(.*)", header)}
-    return {group: table(["Name", "Type", "Meaning"],
-                         ([f"`{name}`", kind.lower(), json.loads(meaning)] for name, kind, meaning in rows
-                          if not name.endswith(DEPRECATED_SUFFIX)))
+    return {group: tables_by_type((name, kind, json.loads(meaning)) for name, kind, meaning in rows
+                                  if not name.endswith(DEPRECATED_SUFFIX))
             for group, rows in groups.items() if rows}
 
 
 def collect_lists(programs: Path) -> dict[str, str]:
-    lists = {name: help_text(programs / name, "--help") for name in ("kvd", "kvgate", "kvdns", "kvcli", "kvcerts")}
+    described: dict[str, str] = {}
+    lists = {name: without_repeats(help_text(programs / name, "--help"), name, described)
+             for name in ("kvd", "kvgate", "kvdns", "kvcerts", "kvcli")}
+    lists["kvcli"] = OPTION_NAMES.sub("", lists["kvcli"])
     lists["kvcli commands"] = kvcli_commands(programs / "kvcli")
     redis, http, dns, metrics = free_ports(4)
     with server(programs / "kvgate", f"--redis={redis}", f"--http={http}"):

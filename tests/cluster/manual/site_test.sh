@@ -12,7 +12,7 @@ mkdir "$TMP/tree"
 must cp -r "$TOP"/{README.md,docs} "$TMP/tree"
 must ln -s "$TOP"/{src,include,proto,scripts,tests} "$TMP/tree"
 pages=$TMP/tree/docs/reference
-sed -i '/--evict-after/d; /`GETDEL`/d; /`hints_waiting` |/{/gauge/d}' "$pages"/{options,commands,metrics}.md
+sed -i '/--evict-after/d; /`GETDEL`/d; /^| `hints_waiting` |/d' "$pages"/{options,commands,metrics}.md
 exits "an outdated list fails the check" 1 'evict-after.*GETDEL.*hints_waiting.*run make manual' generate --check --pages "$pages"
 must generate --pages "$pages"
 check "the generator restores the lists" diff -r "$pages" "$TOP/docs/reference"

@@ -60,6 +60,13 @@ static void data_centres_become_labels_of_one_series(void **state)
 
 #define ROW(name, kind, value, help) {#name, STAT_##kind, help},
 
+static const char *table_of(const char *page, const char *row)
+{
+    while (row > page + 2 && (row[-1] != '\n' || row[-2] != '\n'))
+        row--;
+    return row;
+}
+
 static void the_manual_lists_every_statistic(void **state)
 {
     static const struct {
@@ -75,11 +82,14 @@ static void the_manual_lists_every_statistic(void **state)
     for (size_t i = 0; i < sizeof ROWS / sizeof *ROWS; i++) {
         bool counter = ROWS[i].kind == STAT_COUNTER || ROWS[i].kind == STAT_COUNTER_ONCE_GAUGE;
         char line[256];
-        (void)snprintf(line, sizeof line, "| `%s` | %s | %s |", ROWS[i].name, counter ? "counter" : "gauge",
-                       ROWS[i].help);
+        (void)snprintf(line, sizeof line, "| `%s` | %s |", ROWS[i].name, ROWS[i].help);
+        const char *row = strstr(page, line);
         bool is_deprecated = bytes_starts_with(bytes_str(ROWS[i].help), bytes_str("Deprecated."));
-        if (!strstr(page, line) != is_deprecated)
+        if (!row != is_deprecated)
             fail_msg("docs/reference/metrics.md %s this line: %s", is_deprecated ? "has" : "lacks", line);
+        if (row &&
+            !bytes_starts_with(bytes_str(table_of(page, row)), bytes_str(counter ? "| Counter" : "| Gauge")))
+            fail_msg("docs/reference/metrics.md has this line under the wrong type: %s", line);
     }
 }
 
