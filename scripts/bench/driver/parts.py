@@ -100,7 +100,8 @@ def measure_size(bench: Bench, rows: list[Row], results: Results) -> None:
 
 def measure_ranges(bench: Bench, rows: list[Row], results: Results) -> None:
     silent = Report(as_json=True)  # publish prints all tables at the end.
-    results.ranges = ranges.measure_ranges(bench.but(**ranges.DEFAULTS, seconds=bench.seconds / 20, only="",
+    results.ranges = ranges.measure_ranges(bench.but(**ranges.DEFAULTS, seconds=bench.seconds / 20,
+                                                     only="|".join(ranges.PUBLISHED),
                                                      memory=max(1, 64 * bench.records // 10**6), report=silent))
 
 

@@ -123,11 +123,7 @@ def pages(bench: Bench, stack: ExitStack) -> list[str]:
     blank = [""] * (len(sides) - len(ours))
     times += [["the first range request", *(figure(side, 2) for side in first), *blank],
               ["memory for a node's sorted keys, MiB", *map(order_size, (small, cached, beyond)), *blank]]
-    growth = [[label, figure(ratios(row[1], row[0]), 2), figure(ratios(row[2], row[0]), 2),
-               *([] if bench.alone else [figure(ratios(row[-1], row[3]), 2)])] for label, row in short.items()]
-    return [markdown(["Median time, ms", *sides], times),
-            markdown([f"Time with {many:,} keys, divided by that with {few:,}", "In the cache", "Beyond the cache",
-                      *([] if bench.alone else ["etcd"])], growth)]
+    return [markdown(["Median time, ms", *sides], times)]
 
 
 def puts(bench: Bench, stack: ExitStack) -> list[str]:
@@ -227,6 +223,7 @@ def consistent(bench: Bench, stack: ExitStack) -> list[str]:
 
 
 PARTS = {"pages": pages, "puts": puts, "renewals": renewals, "consistent": consistent}
+PUBLISHED = ("pages", "puts", "consistent")
 
 
 def measure_ranges(bench: Bench) -> list[str]:
@@ -244,14 +241,15 @@ def measure_ranges(bench: Bench) -> list[str]:
             tables = PARTS[name](bench, stack)
         progress(f"{name} took {time.monotonic() - began:.0f} s")
         bench.report.text("\n\n".join(tables) + "\n")
-        paragraphs += tables
+        paragraphs += tables if name in PUBLISHED else []
     return paragraphs
 
 
 def ranges(bench: Bench) -> None:
     """Measures listings in byte order and consistent listings beside etcd, and what they cost puts and renewals.
 
-    docs/benchmarks.md describes the method, and --page replaces the tables of its section. A turn of listings lasts
+    docs/benchmarks.md describes the method, and --page replaces the tables of its section. The page omits the
+    renewals, which count from their scheduled start, beside watchers that run `kvcli follow --exec`. A turn of listings lasts
     --seconds, a turn of puts three times as long, and a turn of renewals eight times. --clients is the number of
     watchers, --memory applies to the nodes whose keys exceed their cache, and --baseline to the puts. At most 5,000
     keys are renewed, and 10,000 listed consistently."""

@@ -108,7 +108,7 @@ else
     equals "it keeps the finished parts" "$tls" "$(saved 'r["tls-get"]')"
     equals "the page has one stamp" 1 "$(grep -c ' at commit ' "$TMP/benchmarks.md")"
     matches "the locks have verdicts" 'after a release \| [1-9].*100 waiters, looping \| [1-9].*(faster|slower|different) \|.*Unfairness' "$(block benchmarks locks)"
-    matches "the ranges are measured beside etcd" 'etcd, 200 keys.*Puts to one node.*With 10 watchers.*Gureum, ms \| etcd, ms' "$(block benchmarks ranges)"
+    matches "the ranges are measured beside etcd" 'etcd, 200 keys.*Puts to one node.*Gureum, ms \| etcd, ms' "$(block benchmarks ranges)"
     matches "the contrast has its table" 'requests answered while it is down \| [0-9.]+ % \| [0-9.]+ %' "$(block benchmarks contrast)"
     equals "both pictures are drawn" 2 "$(cat "$TMP"/images/{availability,healing}.svg | grep -c '</svg>')"
     matches "HTTP is measured beside both stores" 'etcd, per second.*get \| [1-9].*Consul, per second.*get \| [1-9]' "$(block benchmarks http)"
