@@ -21,6 +21,14 @@ static struct msg_change_reply *reply(struct node *n, struct endpoint to, uint64
     return &m->change_reply;
 }
 
+/* A join can queue a levelling pass, which would otherwise look like a change that nobody has asked for. */
+static const char *factor_text(struct node *n, uint32_t target)
+{
+    bool is_reached = target == ring_value_factor(&n->ring->value, 0, true);
+    return arena_printf(&n->out->arena, "replication %u%s", target,
+                        is_reached ? " (comparing the replicas)" : "");
+}
+
 const char *ask_text(struct node *n, const struct ring_change *c)
 {
     struct arena *arena = &n->out->arena;
@@ -33,7 +41,7 @@ const char *ask_text(struct node *n, const struct ring_change *c)
                             c->datacenter[0] ? " datacenter " : "", c->datacenter);
     case RING_REPLICATION:
         if (c->replication.count == 1 && ring_value_datacenters(&n->ring->value) == 1)
-            return arena_printf(arena, "replication %u", c->replication.factors[0].replicas);
+            return factor_text(n, c->replication.factors[0].replicas);
         return arena_printf(arena, "replication %s", replication_format(&c->replication, factors));
     case RING_RECOVER: return "recover";
     case RING_RETIRE: return arena_printf(arena, "retire %s", c->datacenter);
