@@ -261,11 +261,6 @@ bool quorum_proves_absence(const struct quorum *q, position_set answered)
     return count_replicas(q, answered) >= q->cover;
 }
 
-bool quorum_proves_deletion(const struct quorum *q, position_set answered)
-{
-    return quorum_proves_absence(q, answered) || quorum_is_majority(count_nodes(q, answered), q->homes);
-}
-
 bool quorum_is_vetoed_by(const struct quorum *q, position_set set)
 {
     KV_ASSERT(q->veto + majority_of(q->homes) > q->homes);

@@ -147,7 +147,6 @@ bool quorum_settles(const struct quorum *q, position_set holders);
 
 /* Whether the answers of these nodes prove that no row exists, or that no row is newer than a tombstone. */
 bool quorum_proves_absence(const struct quorum *q, position_set answered);
-bool quorum_proves_deletion(const struct quorum *q, position_set answered);
 
 /* Whether no majority can do without these nodes. */
 bool quorum_is_vetoed_by(const struct quorum *q, position_set set);

@@ -136,7 +136,7 @@ void get_judge_quorum_with(struct client *c, uint64_t now_us, struct client_requ
     if (status == KV_OK || r->rules.direct == DIRECT_READ_STATE || (r->flags & KV_ABSENT_VERSION))
         out->stamp = client_public_stamp(d->found.stamp);
     out->ttl_ms = status == KV_OK ? keyed_ttl_ms(c, now_us, r, d->found.expires_hlc) : 0;
-    out->proven = dead && quorum_proves_deletion(&d->quorum, d->acked);
+    out->proven = dead && quorum_proves_absence(&d->quorum, d->acked);
     out->from_homes = true;
     client_request_finish(c, now_us, r, status);
 }

@@ -24,9 +24,9 @@
  * Absent everywhere: all of the N are asked, until N-M+1 homes prove it. A home that is slow is waited for,
  * and the get is `timeout` when it says nothing in time; if homes cannot be reached, a sloppy answer comes
  * without proof (`proven` 0). It still needs a majority of the replicas, or one node that holds the partition, and is otherwise
- * "unavailable" with `no_holder`. A row that may have expired needs the same, because other nodes may have a renewal. Apart from that, a
- * tombstone or an expired row is a row that was found: not_found, and `proven` if R is a majority. isolation.h has the gets that
- * find the row of a round.
+ * "unavailable" with `no_holder`. A row that may have expired needs the same, because other nodes may have a renewal. Apart
+ * from that, a dead row is a row that was found: not_found, and `proven` if enough homes have answered. isolation.h has the
+ * gets that find the row of a round.
  *
  * Only "unavailable" means that no write was sent. Once a member was sent anything, too few answers are a
  * "timeout", given before the deadline when no member is left that could answer. The exception: when every

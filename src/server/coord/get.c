@@ -218,7 +218,7 @@ void get_answer(struct coord *c, const struct step *t, struct request *r)
         if (row_is_dead(&visible, r->began_hlc)) {
             row = r->wants_state ? row_ref(&r->row) : row_absent();
             status = KV_E_NOT_FOUND;
-            proven = quorum_proves_deletion(&r->quorum, sure(r));
+            proven = quorum_proves_absence(&r->quorum, sure(r));
         } else {
             row = row_ref(&r->row);
         }

@@ -48,6 +48,22 @@ static void absence_needs_holder(struct run *r)
 }
 SCENARIO(absence_needs_holder, 5, "all replicas of a key die, and a get cannot know whether the key exists");
 
+static void fallbacks_prove_nothing(struct run *r)
+{
+    uint32_t at[PREFERENCE_MAX];
+    places_of(r, "k", at);
+    rest(r, 3000);
+    crash(r, at[0]);
+    rest(r, 100);
+    expect(r, del(r, "k", false) == KV_OK, "a delete succeeds");
+    expect(r, get(r, "k", false, NULL) == KV_E_NOT_FOUND && was_proven(r), "two replicas prove the absence");
+    crash(r, at[1]);
+    rest(r, 100);
+    expect(r, get(r, "k", false, NULL) == KV_E_NOT_FOUND && !was_proven(r),
+           "one replica and a fallback node do not");
+}
+SCENARIO(fallbacks_prove_nothing, 5, "a deleted key loses the majority of its replicas");
+
 static void expiry_needs_holder(struct run *r)
 {
     uint32_t at[PREFERENCE_MAX];

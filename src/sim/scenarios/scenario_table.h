@@ -118,6 +118,7 @@
     X(old_ring_routes_request)       \
     X(late_lock_after_commit)        \
     X(absence_needs_holder)          \
+    X(fallbacks_prove_nothing)       \
     X(expiry_needs_holder)           \
     X(session_finds_expired_copy)    \
     X(absence_after_refill)          \
