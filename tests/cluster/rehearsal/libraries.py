@@ -60,6 +60,10 @@ class Tickets(PythonApplication):
         super().__init__()
         self.numbers = itertools.count()
 
+    def can_run(self, cluster):
+        """The gateways of the previous release refuse the package's strict and conditional writes."""
+        return cluster.has_new_gateway
+
     def step(self, db):
         key = f"ticket/{next(self.numbers)}"
         issued = db.put(key, "issued", ttl=self.TTL_S, strict=True)

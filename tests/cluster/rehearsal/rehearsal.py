@@ -33,6 +33,8 @@ LOCK_NODES = (2, LOST, 5)
 
 
 class Production(Machines):
+    has_new_gateway = False
+
     def gateways(self):
         return [*self.members, OLD_GATEWAY]
 
@@ -104,6 +106,7 @@ def upgrade(cluster, traffic):
     cluster.shell('ln -sf "$KV_BIN"/{kvd,kvgate} "$INSTALLED_BIN"')
     for node in cluster.members:
         restart(cluster, traffic, node)
+        cluster.has_new_gateway = True
         traffic.carry(MINUTE_S / 2)
     cluster.settle()
     cluster.require_release(NEW)
