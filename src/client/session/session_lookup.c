@@ -431,6 +431,7 @@ static void answered(struct client *c, uint64_t now_us, struct session_waiter *w
     } else if (l->step != STEP_OVER) {
         bool taken = take_row(c, l, r);
         MUTANT(expiry_late_in_session, l->result.hlc = max_u64(l->result.hlc, client_clock_peek(&c->clock, now_us)));
+        MUTANT(expiry_late_in_session, l->has_holder = true); /* A search of the replicas would hide this bug. */
         l->unanswered += !taken;
         if (taken || l->step <= STEP_MAJORITY) {
             unused = l->result.source;
