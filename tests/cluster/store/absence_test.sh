@@ -51,4 +51,10 @@ for node in n1 n4; do
             "$(for_keys 60 "$write" | kvcli --via $node --json | count '^\{"status":"ok"')"
     done
 done
+
+deleted_keys() { for_keys 60 "get old/& $1" | kvcli --via n4 --json | grep '"proven":true' | grep -o 'old/[0-9]*' | sort; }
+with_majority=$(deleted_keys --strict)
+proves_only_those() { [ "$(deleted_keys '')" = "$with_majority" ]; }
+between "some deleted keys have a majority on one side" 1 "$(wc -l <<<"$with_majority")" 59
+soon "their tombstones prove the absence, and those on fallback nodes do not" 60 proves_only_those
 done_testing
