@@ -249,10 +249,10 @@ def ranges(bench: Bench) -> None:
     """Measures listings in byte order and consistent listings beside etcd, and what they cost puts and renewals.
 
     docs/benchmarks.md describes the method, and --page replaces the tables of its section. The page omits the
-    renewals, which count from their scheduled start, beside watchers that run `kvcli follow --exec`. A turn of listings lasts
-    --seconds, a turn of puts three times as long, and a turn of renewals eight times. --clients is the number of
-    watchers, --memory applies to the nodes whose keys exceed their cache, and --baseline to the puts. At most 5,000
-    keys are renewed, and 10,000 listed consistently."""
+    renewals, which count from their scheduled start, beside watchers that run `kvcli follow --exec`. A turn of
+    listings lasts --seconds, a turn of puts three times as long, and a turn of renewals eight times. --clients is
+    the number of watchers, --memory applies to the nodes whose keys exceed their cache, and --baseline to the puts.
+    At most 5,000 keys are renewed, and 10,000 listed consistently."""
     if bench.page and bench.only:
         raise UsageError("--page replaces the tables of all parts, so it cannot be combined with --only")
     if bench.page and not block_pattern("ranges").search(bench.page.read_text()):

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # A cluster that grows beyond its even replication factor compares its replicas, and half of them then make a scan complete.
+# shellcheck disable=SC2317 # The helpers of lib.sh call the functions.
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # A stored key is never reported absent, through any interface, while three of five nodes are down. Writes that read first
 # stay available on both sides of a network partition.
+# shellcheck disable=SC2317 # The helpers of lib.sh call the functions.
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
 . "$(dirname "$0")/../lib.sh"
 
