@@ -20,6 +20,8 @@ struct duplicate {
     struct list link;
     struct bank_client *client;
     struct message message;
+    uint8_t keys
+        []; /* The request's key, and then the primary key of its lock. Either may be a private primary. */
 };
 
 uint32_t bank_key_number(struct bytes key)
@@ -70,19 +72,20 @@ static void fire_duplicate(struct sim *s, struct sim_timer *t)
     free_duplicate(s, d);
 }
 
-static struct bytes lasting_key(struct bytes key)
+static struct bytes copy_key(uint8_t *to, struct bytes key)
 {
-    return key.len ? bytes_str(bank_keys[bank_key_number(key)]) : key;
+    return key.len ? bytes_of(memcpy(to, key.data, key.len), key.len) : key;
 }
 
 static void duplicate_later(struct bank_client *c, const struct message *m)
 {
     struct sim *s = c->bank->sim;
-    struct duplicate *d = sim_must(calloc(1, sizeof *d));
+    struct bytes key = m->request.key, primary = m->request.lock.primary;
+    struct duplicate *d = sim_must(calloc(1, sizeof *d + key.len + primary.len));
     *d = (struct duplicate){.timer = {.fire = fire_duplicate, .embedded = true}, .client = c, .message = *m};
     d->message.id = UNUSED_ID;
-    d->message.request.key = lasting_key(m->request.key);
-    d->message.request.lock.primary = lasting_key(m->request.lock.primary);
+    d->message.request.key = copy_key(d->keys, key);
+    d->message.request.lock.primary = copy_key(d->keys + key.len, primary);
     d->message.request.row = row_ref(&m->request.row);
     list_push_back(&c->bank->duplicates, &d->link);
     sim_schedule(s, &d->timer, s->now_us + draw_delay_us(s));
