@@ -21,16 +21,10 @@ bool quorum_is_resizing(const struct ring *ring)
     return last && (last->from == RING_NOBODY || last->to == RING_NOBODY);
 }
 
-/* The number follows the factor, and follows the members while there are no more of them than the factor. */
-static bool replica_count_may_have_varied(const struct ring_value *v)
-{
-    return v->datacenter_count > 0 || (v->epoch > 1 && ring_value_datacenter_size(v, 0, true) <= v->replicas);
-}
-
 bool quorum_needs_levelling(const struct ring_value *before, const struct ring_value *after)
 {
-    return after->replicas % 2 == 0 && !before->datacenter_count && replica_count_may_have_varied(before) &&
-           !replica_count_may_have_varied(after);
+    return after->replicas % 2 == 0 && !before->datacenter_count && ring_homes_may_have_varied(before) &&
+           !ring_homes_may_have_varied(after);
 }
 
 /* A majority of another number of replicas can be just half of the present ones: 3 of 5 become 3 of 6. The other half
@@ -43,7 +37,7 @@ struct quorum quorum_of_ring(const struct ring *ring, struct quorum_level level)
     struct quorum q = quorum_among(scope_homes(ring, level.scope), level.size);
     q.access = level.access;
     q.sloppy = level.sloppy;
-    if (q.homes % 2 == 0 && (quorum_is_resizing(ring) || replica_count_may_have_varied(v)) &&
+    if (q.homes % 2 == 0 && (quorum_is_resizing(ring) || ring->homes_may_have_varied) &&
         (level.scope == SCOPE_GLOBAL || v->phase != RING_STABLE))
         q.cover = (uint8_t)majority_of(q.homes);
     if (quorum_is_resizing(ring))

@@ -43,6 +43,11 @@ static int fill(struct ring *r, const struct ring *earlier)
     return use_lists(r);
 }
 
+bool ring_homes_may_have_varied(const struct ring_value *v)
+{
+    return v->datacenter_count > 0 || (v->epoch > 1 && ring_value_datacenter_size(v, 0, true) <= v->replicas);
+}
+
 int ring_create_after(const struct ring_value *value, const struct ring *earlier, struct ring **out)
 {
     *out = NULL;
@@ -61,6 +66,7 @@ int ring_create_after(const struct ring_value *value, const struct ring *earlier
     }
     for (uint32_t i = 0; i < r->homes; i++)
         r->local_homes[r->value.members[r->table[i]].datacenter]++;
+    r->homes_may_have_varied = ring_homes_may_have_varied(value);
     r->hash = ring_value_hash(value);
     *out = r;
     return KV_OK;

@@ -65,7 +65,12 @@ struct ring {
                                 not */
     uint32_t *owned; /* partitions that each member is a home of (STABLE), or will be (else), by index */
     uint8_t local_homes[DATACENTERS_MAX]; /* The read homes of a partition in each data centre. */
+    bool homes_may_have_varied; /* The result of ring_homes_may_have_varied, which every quorum needs. */
 };
+
+/* Whether a partition may have had another number of homes under an earlier ring. That number follows the factor, and follows the
+ * members while there are no more of them than the factor. */
+bool ring_homes_may_have_varied(const struct ring_value *v);
 
 /* Copies the value and computes the table. KV_E_INVALID (ring_value_check), KV_E_NO_MEMORY. */
 int ring_create(const struct ring_value *value, struct ring **out);
