@@ -493,7 +493,8 @@ void peers_message(struct node *n, struct peer *p, struct message *m)
     if (p->up) {
         if (m->type != MSG_WELCOME || welcome_is_too_old(&m->welcome))
             return;
-        timing_measured(n, p, id_serial(m->id));
+        if (m->id) /* A WELCOME without an id is an announcement, which answers no HELLO. */
+            timing_measured(n, p, id_serial(m->id));
         hlc_compare(n, p, m); /* as it was asked to by ask_time */
         stores_acknowledged(n, p, m->welcome.durable);
         learn_copies(n, p, &m->welcome);

@@ -5,6 +5,7 @@
 #include "base/number.h"
 #include "sim/run_internal.h"
 #include "sim/scenarios/writer.h"
+#include "sim/world/look.h"
 
 #define COUNTERS    12u
 #define PAUSE_MS    300u  /* The mean time between two requests of a caller. */
@@ -165,3 +166,19 @@ static void needed_replica_is_late(struct run *r)
     expect(r, answered >= 4, "a strict get waits for a late replica that can answer within its timeout");
 }
 SCENARIO(needed_replica_is_late, 5, "a strict get needs a replica whose messages take more than a second");
+
+/* If the replicas took each other for late, each would propose by itself, and on a slow network none would finish. */
+static void announcer_is_prompt(struct run *r)
+{
+    rest(r, 5000);
+    say(r, "after a write with a quorum of one, the replicas announce that their condition has changed");
+    expect(r, put_once(r, "key", "value") == KV_OK, "the put succeeds");
+    for (uint32_t ms = 0; ms < 3000 && !run_failed(r); ms += 10) {
+        rest(r, 10);
+        for (uint32_t node = 1; node <= r->founders; node++)
+            for (uint32_t peer = 1; peer <= r->founders; peer++)
+                expect(r, !sim_look_takes_for_late(sim_node(r->sim, node), sim_member(r->sim, peer)),
+                       "no node takes a peer for late");
+    }
+}
+SCENARIO(announcer_is_prompt, 5, "an announcement is not mistaken for the late answer to a ping");

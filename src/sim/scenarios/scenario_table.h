@@ -112,6 +112,7 @@
     X(proposer_is_far)               \
     X(proposer_answers_late)         \
     X(needed_replica_is_late)        \
+    X(announcer_is_prompt)           \
     X(rival_coordinators)            \
     X(forwarded_requests)            \
     X(new_ring_spoils_round)         \

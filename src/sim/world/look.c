@@ -73,6 +73,11 @@ bool sim_look_reaches(const struct node *n, uint32_t member)
     return n->coord && coord_peer_reachable(n->coord, member);
 }
 
+bool sim_look_takes_for_late(const struct node *n, uint32_t member)
+{
+    return n->coord && coord_peer_is_late(n->coord, member);
+}
+
 int64_t sim_look_lead_ms(const struct node *n)
 {
     return n->hlc.ahead_ms;

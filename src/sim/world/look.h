@@ -17,6 +17,7 @@ enum member_state sim_look_sees(const struct node *n, uint32_t member);
 /* What orders the beliefs of a member: newer ones are larger. False: it is not known. */
 bool sim_look_belief(const struct node *n, uint32_t member, uint64_t *generation, uint32_t *incarnation);
 bool sim_look_reaches(const struct node *n, uint32_t member);
+bool sim_look_takes_for_late(const struct node *n, uint32_t member);
 
 /* How far the node takes its wall clock to be ahead of its peers'. */
 int64_t sim_look_lead_ms(const struct node *n);
