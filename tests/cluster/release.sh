@@ -28,3 +28,8 @@ restart_with() {
     install_programs "$1"
     must cluster start "$2"
 }
+
+# start_node_with_tls BIN: runs the node of tests/release/access in the current directory. It needs a private network.
+start_node_with_tls() {
+    start_job "$1/kvd" --name n1 --listen 127.0.0.1:7600 --initial n1=127.0.0.1:7600 --replicas 1 --data data --tls-dir n1 2>log
+}

@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
-# Records the data directories that a release leaves after a crash, for two tests in tests/cluster/operations:
+# Records the data directories that a release leaves after a crash, for three tests in tests/cluster/operations:
 #
 #   nodes/VERSION.tar.gz      a single replica, for released_data_test.sh
 #   clusters/VERSION.tar.xz   four nodes with every kind of data that the release has, for released_cluster_test.sh
+#   access/VERSION.tar.gz     an authority, its client files, and a node with their access list, for released_access_test.sh
 #
 # usage: tests/release/record.sh VERSION COMMIT
 
@@ -23,6 +24,7 @@ old_cluster() { "$OLD/../../scripts/cluster.sh" "$@" --dir "$DIR"; }
 since() { printf '%s\n' "$1" "$VERSION" | sort -VC; }
 programs=(kvd kvcli)
 ! since 0.3.0 || programs+=(kvgate kvdns)
+! since 0.9.0 || programs+=(kvcerts)
 use_release "the data is recorded" "$2" "${programs[@]}"
 
 # archive NAME DIRECTORY FILE...: RocksDB's text logs are no data.
@@ -63,6 +65,23 @@ old dump plain/ >"$DIR/n1/plain.tsv" || die "the release lists its keys"
 must old_cluster kill 1
 archive "nodes/$VERSION.tar.gz" "$DIR/n1" data plain.tsv
 must old_cluster down
+
+# ---- access ----
+
+if since 0.9.0; then
+    mkdir "$TMP/access" && cd "$TMP/access" || exit
+    must "$OLD/kvcerts" init --days 3650 # The certificates last a hundred years.
+    must "$OLD/kvcerts" node n1 127.0.0.1
+    cp -rL keys/n1 n1 # This copy gets no revocation list, so the node learns of revocations only from its access list.
+    start_node_with_tls "$OLD"
+    await 30 "$OLD/kvcerts" sync --nodes 127.0.0.1:7600
+    for name in stays leaves; do must "$OLD/kvcerts" grant $name --role write; done
+    KV_NODES=127.0.0.1:7600 KV_CLIENT_FILE=leaves.client must old put greeting hello
+    must "$OLD/kvcerts" revoke leaves
+    kill -KILL "$job" && wait "$job" 2>/dev/null
+    archive "access/$VERSION.tar.gz" . keys n1 data {stays,leaves}.client
+    cd "$TOP" || exit
+fi
 
 # ---- a cluster ----
 
@@ -146,6 +165,10 @@ xack paged/stream workers 1-1
 COMMANDS
     exits "the collections are paged" 0 ' 5 whole' old collections check
 fi
+if since 0.9.0; then
+    # shellcheck disable=SC2016 # The shell of the lock's holder expands the token.
+    must old lock released -- sh -c '"$0" put released-token "$KV_LOCK_TOKEN"' "$OLD/kvcli"
+fi
 
 # n3 misses the remaining writes, so the other nodes keep hints. The restart of n1 moves its rows into tables.
 must old_cluster stop 1
@@ -158,6 +181,8 @@ must old load "$TMP/new.tsv"
 seq -f 'del key/%.0f' 21 30 | must old
 # The nodes resolve abandoned locks within seconds, so these are the last writes.
 if since 0.4.0; then
+    # Such a series makes the gateway lock private primaries.
+    ! since 0.9.0 || seq 20 | sed 's|.*|mset series/1 & series/2 &|' | redis
     ! since 0.6.0 || abandon commit large 120
     for step in first-lock locks commit writes; do abandon $step $step 2; done
     between "the nodes hold locks" 10 "$(total_of locks_held)" 1000

@@ -98,6 +98,8 @@ check_transactions() {
     for step in first-lock locks; do has "a transaction that was abandoned after its $step is aborted" '2 old' values "$step"/{1,2}; done
     for step in commit writes; do has "a transaction that was abandoned after its $step is applied" '2 new' values "$step"/{1,2}; done
     ! since 0.6.0 || has "so is one with a long commit record" '120 new' values large/{1..120}
+    ! since 0.9.0 || has "a series with private primaries has left its last values" '2 20' values series/{1,2}
+    ! since 0.9.0 || has "and no other key" 'series/1 series/2' sorted kvcli scan series/
     check "$version: a new transaction builds on them" kvcli txn if locks/1 = old if commit/1 = new put locks/1 today put commit/1 today
 }
 
@@ -116,7 +118,14 @@ check_paged_collections() {
     has "a paged list grows" "101 $(elements) today" redis <<<$'rpush paged/list today\nlrange paged/list 0 -1'
 }
 
-for version in $(sed -n 's/^| \([0-9.]*\) | `.*/\1/p' "$TOP/docs/changelog.md"); do
+check_lock() {
+    local token
+    token=$(kvcli get released-token)
+    exits "$version: a released lock has its token" 0 "token=${token:-none} " kvcli get released
+    between "$version: the next holder gets a higher one" $((token + 1)) "$(kvcli lock released -- printenv KV_LOCK_TOKEN)" $((1 << 53))
+}
+
+for version in $(sed -n 's/^| \([0-9.]*\) | .*/\1/p' "$TOP/docs/changelog.md"); do
     open_cluster
     check_hints
     check_plain_keys
@@ -131,6 +140,7 @@ for version in $(sed -n 's/^| \([0-9.]*\) | `.*/\1/p' "$TOP/docs/changelog.md");
     fi
     ! since 0.6.0 || check_paged_collections
     ! since 0.7.0 || equals "$version: n2 uses its recorded index" '2 0' "$(stat_of 2 index_state) $(grep -c index_building "$(log_of 2)")"
+    ! since 0.9.0 || check_lock
     must cluster down
 done
 done_testing

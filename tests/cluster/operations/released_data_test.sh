@@ -8,7 +8,7 @@ nodes_only
 ARCHIVES=$TOP/tests/release/nodes
 since() { printf '%s\n' "$1" "$version" | sort -VC; }
 
-for version in $(sed -n 's/^| \([0-9.]*\) | `.*/\1/p' "$TOP/docs/changelog.md"); do
+for version in $(sed -n 's/^| \([0-9.]*\) | .*/\1/p' "$TOP/docs/changelog.md"); do
     check "$version of the changelog has an archive" test -e "$ARCHIVES/$version.tar.gz"
 done
 
