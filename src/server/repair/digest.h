@@ -36,11 +36,11 @@ static inline uint32_t digest_stamp(struct stamp stamp, uint64_t salt)
     return leaf_short(stamp.hlc + hash64_mix(stamp.origin), salt);
 }
 
-/* Whether a row is left to the write that is still under way. That write may lack operations which a replica has merged
- * into its row, and a busy key would never be repaired. So a mergeable row is never left out. */
+/* Whether a row is left to the write that is still under way. That is right only if the write replaces all older ones. The write of a
+ * mergeable row may lack operations that a replica has merged, and that of a wrapped row may lack a put beneath its ballot. */
 static inline bool row_is_in_flight(const struct row *row, uint64_t until_hlc)
 {
-    return row->stamp.hlc > until_hlc && !row_is_mergeable(row);
+    return row->stamp.hlc > until_hlc && !row_is_mergeable(row) && !(row->flags & ROW_WRAPPED);
 }
 
 /* ---- The digests that a peer sent, and what follows for the rows here ---- */

@@ -87,6 +87,25 @@ static void rows_are_judged(void **state)
     }
 }
 
+/* A lock or a rewrite renews the stamp but not the value, so an older put may be missing beneath it. */
+static void a_young_wrapped_row_is_compared(void **state)
+{
+    const struct said said = said_of("put there", 1);
+    struct page_entry here[] = {row_of("put there", 100), row_of("put here", 100)};
+    struct digest_set set;
+    enum digest_verdict verdicts[2];
+    uint32_t indexes[2];
+    struct blob *blob = say(&said, 1, 1);
+    here[0].row.flags = ROW_ROUND_FLAGS | ROW_WRAPPED;
+    here[1].row.flags = ROW_ROUND_FLAGS | ROW_WRAPPED | ROW_OVERLAID;
+    assert_int_equal(digest_set_init(&set, blob, false), KV_OK);
+    digest_set_judge(&set, here, 2, 1, 99, verdicts, indexes);
+    assert_int_equal(verdicts[0], DIGEST_CONFLICT);
+    assert_int_equal(verdicts[1], DIGEST_MISSING);
+    digest_set_deinit(&set);
+    blob_unref(blob);
+}
+
 /* Of two keys that look alike the one that is there is found, and the other is missing: not the first taken
  * for an older version of the other. */
 static void keys_that_look_alike_are_told_apart(void **state)
@@ -272,6 +291,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_root_stands_for_all_leaves),
         cmocka_unit_test(rows_are_judged),
+        cmocka_unit_test(a_young_wrapped_row_is_compared),
         cmocka_unit_test(keys_that_look_alike_are_told_apart),
         cmocka_unit_test(a_set_may_name_keys_only),
         cmocka_unit_test(sets_are_bounded),
