@@ -206,10 +206,19 @@ static bool awaits_displaced_home(const struct view *w, uint64_t dead_us)
     return false;
 }
 
+static bool holds_up_factor(const struct view *w)
+{
+    for (uint32_t i = 1; i < w->v->queue_count; i++)
+        if (ring_factor_is_target(&w->v->queue[i]))
+            return true;
+    return false;
+}
+
 /* A member that has been given up stays out until the change ends, even if it is running again. A change that then waits for
- * a second member would keep both from their partitions. An undo does not help after a SWITCH, because the first member would
+ * a second member would keep both from their partitions. A queued change of factor would wait as well, although it may be the very
+ * reason why the member cannot be given up (view_can_do_without). An undo does not help after a SWITCH, because the first member would
  * lose its store (see settle in ring/step.c). It also must not bring back a member that the change is there to take out. */
-static bool excludes_while_it_waits(const struct view *w)
+static bool blocks_while_it_waits(const struct view *w)
 {
     bool excludes = false;
     uint64_t patience_us = RING_UNDO_US;
@@ -220,7 +229,7 @@ static bool excludes_while_it_waits(const struct view *w)
         excludes = excludes || view_is_excluded(w, i);
         patience_us = view_waits_outside(w, i) ? RING_BLOCKING_US : patience_us;
     }
-    return excludes && !w->v->switched &&
+    return (excludes || holds_up_factor(w)) && !w->v->switched &&
            (awaits_displaced_home(w, patience_us) || view_missing_source(w, patience_us));
 }
 
@@ -237,7 +246,7 @@ static bool factor_waits_in_queue(const struct view *w)
 
 static bool old_home_lost(const struct view *w)
 {
-    return excludes_while_it_waits(w) || factor_waits_in_queue(w) ||
+    return blocks_while_it_waits(w) || factor_waits_in_queue(w) ||
            (ring_factor_is_target(&w->v->queue[0]) && view_missing_source(w, RING_UNDO_US));
 }
 

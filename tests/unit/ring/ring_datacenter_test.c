@@ -508,6 +508,27 @@ static void a_site_keeps_its_last_member_when_the_successor_fails_to_join(void *
     bench_end(&b);
 }
 
+/* The dead member may have the only copy of a local write, so it cannot be excluded once its site is to be emptied. */
+static void a_join_that_waits_makes_way_for_a_change_of_factor(void **state)
+{
+    (void)state;
+    struct bench b = bench_of(4);
+    start_nodes(&b, "ap", 2);
+    ask(&b, factors("ap=1"));
+    run(&b);
+    ask(&b, join_in(&b, "ap"));
+    assert_step(&b, RING_BEGIN);
+    ask(&b, factors("ap=0"));
+    b.dead_us[5] = RING_GIVE_UP_US;
+    assert_step(&b, RING_WAIT);
+    b.dead_us[5] = LONG_AGO_US;
+    assert_step(&b, RING_UNDO);
+    assert_step(&b, RING_WAIT);
+    assert_int_equal(value(&b)->phase, RING_STABLE);
+    assert_int_equal(ring_value_target(value(&b), 1), 0);
+    bench_end(&b);
+}
+
 static void a_pass_waits_for_a_dead_member_and_resumes(void **state)
 {
     (void)state;
@@ -611,6 +632,7 @@ int main(void)
         cmocka_unit_test(a_pass_that_waits_for_a_departing_replica_lets_other_changes_go_first),
         cmocka_unit_test(a_retirement_waits_in_the_queue_for_a_source_of_its_salvage),
         cmocka_unit_test(a_site_keeps_its_last_member_when_the_successor_fails_to_join),
+        cmocka_unit_test(a_join_that_waits_makes_way_for_a_change_of_factor),
         cmocka_unit_test(a_pass_waits_for_a_dead_member_and_resumes),
         cmocka_unit_test(replicas_move_between_sites_within_the_limit),
         cmocka_unit_test(what_cannot_work_is_refused),
