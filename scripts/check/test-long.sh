@@ -90,7 +90,7 @@ install_for() { # PART
     checks) groups=(web playground site) ;;
     container) groups=(deb container) ;;
     kubernetes) groups=(deb debootstrap kubernetes) ;;
-    benchmarks) groups=(web kvrocks etcd) ;;
+    benchmarks) groups=(web kvrocks etcd benchmarks) ;;
     hosts) groups=(web) ;;
     packaging) groups=(deb kubernetes) ;;
     cluster) groups=(web dns-servers prometheus locales contrast regions) ;;

@@ -22,7 +22,7 @@ mkdir "$TMP/no-tools"
 ln -s "$(python3 -c 'import sys; print(sys.executable)')" "$TMP/no-tools/python3"
 ln -s "$(type -P bash)" "$(type -P dirname)" "$(type -P readlink)" "$TMP/no-tools"
 without_tools() { PATH=$TMP/no-tools benchmarks "$@"; }
-exits "the missing programs of all parts are named" 1 'not installed: node.*not installed: pgrep' without_tools
+exits "the missing programs of all parts are named" 1 'not installed: gnuplot.*not installed: pgrep' without_tools
 check "and nothing is measured before that" test ! -e "$TMP/results.json"
 
 if ! command -v redis-check-rdb >/dev/null && ! PATH=$PATH:$TOP/build/valkey/bin command -v valkey-server >/dev/null; then
