@@ -20,8 +20,7 @@ struct duplicate {
     struct list link;
     struct bank_client *client;
     struct message message;
-    uint8_t keys
-        []; /* The request's key, and then the primary key of its lock. Either may be a private primary. */
+    uint8_t keys[]; /* The request's key, and then the primary key of its lock. */
 };
 
 uint32_t bank_key_number(struct bytes key)
