@@ -8,7 +8,7 @@ usage: pubsub.py commands PUBLISHER_PORT SUBSCRIBER_PORT
        pubsub.py turns PORT GATEWAY_PID
        pubsub.py fanout PORT PASSWORD [TLS_AUTHORITY]
        pubsub.py slow SMALL_PORT HTTP_PORT
-       pubsub.py faults CLUSTER_SH DIR PORT PORT PORT
+       pubsub.py faults CLUSTER_SH DIR PORT,PORT,PORT HTTP_PORT,HTTP_PORT,HTTP_PORT
        pubsub.py access PORT LIMITED_PORT READ_ONLY_PORT PASSWORD
 
 `slow` needs a gateway with little --memory. In `access`, the second gateway's certificate and the user `app` are
@@ -335,16 +335,22 @@ def slow(port, http_port):
     check("the metrics count the remaining subscription", metric(http_port, "pubsub_subscriptions"), 1)
 
 
-def faults(cluster_sh, directory, *ports):
+def faults(cluster_sh, directory, ports, http_ports):
     def cluster(*words):
         subprocess.run([cluster_sh, *words, "--dir", directory], check=True, stdout=subprocess.DEVNULL)
 
     def counted(conn, channel, count):
         return soon(lambda: conn.call("PUBSUB", "NUMSUB", channel)[1] == count)
 
+    def wait_for_direct_links():
+        """Counts also travel on a detour, which loses its messages in flight when the link returns."""
+        assert soon(lambda: all(metric(port, "peer_links") == 2 for port in http_ports.split(",")))
+        assert all(counted(conn, "f", 3) for conn in p)
+
+    ports = ports.split(",")
     p = [connect(port) for port in ports]
     s = [subscriber(port, "SUBSCRIBE", "f") for port in ports]
-    assert all(counted(conn, "f", 3) for conn in p)
+    wait_for_direct_links()
 
     cluster("partition", "1,2/3")
     check("each side of a partition counts its own subscribers", [counted(p[0], "f", 2), counted(p[2], "f", 1)],
@@ -358,7 +364,7 @@ def faults(cluster_sh, directory, *ports):
     check("after it heals, the subscriptions made meanwhile are counted",
           soon(lambda: len(p[0].call("PUBSUB", "CHANNELS", "many/*")) == len(names)) and counted(p[2], "f", 3), True)
     many.close()
-    assert counted(p[1], "f", 3)
+    wait_for_direct_links()
     for publisher in p:
         publisher.call("PUBLISH", "f", "healed")
         check("and a message reaches all gateways", [conn.read()[-1] for conn in s], [b"healed"] * 3)
@@ -376,7 +382,7 @@ def faults(cluster_sh, directory, *ports):
         check("and its subscribers are no longer counted", counted(p[0], "f", 2), True)
     finally:
         os.kill(paused, signal.SIGCONT)
-    assert counted(p[0], "f", 3)
+    wait_for_direct_links()
     p[0].call("PUBLISH", "f", "resumed")
     check("its subscribers receive messages again when it resumes", s[2].read()[-1], b"resumed")
 

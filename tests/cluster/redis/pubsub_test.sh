@@ -30,7 +30,8 @@ else
     skip "Django Channels" "python3-channels-redis is not installed"
 fi
 
-pubsub faults "$TOP/scripts/cluster.sh" "$DIR" "$(redis_port 1)" "$(redis_port 2)" "$(redis_port 3)"
+pubsub faults "$TOP/scripts/cluster.sh" "$DIR" "$(redis_port 1),$(redis_port 2),$(redis_port 3)" \
+    "$(http_port 1),$(http_port 2),$(http_port 3)"
 
 if [ -e "${KV_BIN%/*}/node/node_modules/@socket.io/redis-adapter" ]; then
     ln -s "${KV_BIN%/*}/node/node_modules" "$TMP/node_modules"
