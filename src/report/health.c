@@ -417,8 +417,8 @@ void health_requests_line(const struct kv_status *s, struct buf *out)
         return;
     int margin = quorums_strict_margin(s);
     buf_printf(out,
-               "\nget and put work while any %u nodes are up; strict and conditional requests need %u of a "
-               "key's %u replicas, so they ",
+               "\nput works while any %u nodes are up, and get if one of them holds the key; strict and "
+               "conditional requests need %u of a key's %u replicas, so they ",
                h.majority, h.majority, h.replicas);
     if (margin > 0)
         buf_printf(out, "survive the loss of %d more %s", margin,

@@ -91,7 +91,7 @@ static void put_requests(const struct kv_status *s, struct data_health h, struct
         buf_printf(out, "all kinds work");
     else if (ready == READY_FOR_BOTH)
         buf_printf(out, "%s; strict and conditional requests may fail",
-                   h.fewest ? "put and get work" : "put works; get may miss keys");
+                   h.fewest ? "put and get work" : "put works; get may fail");
     else if (ready == READY_FOR_ONE)
         buf_printf(out, "get works; writes fail, because too few nodes have free disk space");
     else

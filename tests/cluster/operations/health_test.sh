@@ -8,7 +8,7 @@ up health
 readyz() { curl -s -m 10 -w '%{http_code}' "http://127.0.0.1:$(http_port "$1")/readyz"; }
 has_locally() { [ "$(kvcli --via "$1" get --local "$2")" = "$3" ]; }
 
-soon_exits "a new cluster is healthy" 0 '^every key has 3 replicas: any 2 nodes may die, and nothing is lost.get and put work .* survive the loss of 1 more node$' kvcli health
+soon_exits "a new cluster is healthy" 0 '^every key has 3 replicas: any 2 nodes may die, and nothing is lost.put works .* and get if one of them holds the key; .* survive the loss of 1 more node$' kvcli health
 soon_exits "one node can be stopped" 0 '^n1 can be stopped' kvcli health --ok-to-stop n1
 exits "two nodes cannot" 5 '^n1, n2 cannot be stopped: [0-9]+ of 4096 partitions would have no quorum' \
     kvcli health --ok-to-stop n1 n2

@@ -16,7 +16,7 @@ must kvcli load "$TMP/keys.tsv"
 
 must cluster kill 2
 soon "the others set it aside" 60 ring_is n2 aside
-soon_exits "health says so" 0 '^n2 is evicted; every key has 3 replicas: any 2 nodes may die, and nothing is lost.get and put work .* survive the loss of 1 more nodenext: .*kvcli node remove n2$' kvcli health
+soon_exits "health says so" 0 '^n2 is evicted; every key has 3 replicas: any 2 nodes may die, and nothing is lost.put works .* and get if one of them holds the key; .* survive the loss of 1 more nodenext: .*kvcli node remove n2$' kvcli health
 must cluster kill 4
 must cluster wait dead 4
 exits "another dies, and strict gets find every key" 0 "^3000 equal, 0 different or failed, 0 missing" kvcli --strict check "$TMP/keys.tsv"

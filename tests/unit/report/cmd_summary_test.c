@@ -57,7 +57,7 @@ static void requests_need_their_quorums(void **state)
     (void)state;
     says(cluster(1, 2), SUMMARY_REQUESTS, "all kinds work");
     says(cluster(3, 0), SUMMARY_REQUESTS,
-         "put works; get may miss keys; strict and conditional requests may fail");
+         "put works; get may fail; strict and conditional requests may fail");
     says(cluster(4, 1), SUMMARY_REQUESTS, "put and get fail, because they need 2 nodes");
     struct kv_status s = cluster(3, 1);
     problems[0] = KV_PROBLEM_DISK_FULL;
