@@ -90,7 +90,7 @@ bench: $(call unless-help,all) ## benchmark a temporary five-node cluster; ARGS=
 bench-peers: $(call unless-help,all) ## run the same benchmark on Redis, Redis Cluster and etcd, if they are installed; takes ARGS
 	@scripts/bench.sh peers $(OUT) $(ARGS)
 
-benchmarks: $(call unless-help,all) ## measure every table of docs/benchmarks.md and README.md again, in about 80 minutes; takes ARGS=--help
+benchmarks: $(call unless-help,all) ## measure every table of docs/benchmarks.md and README.md again, in about 90 minutes; takes ARGS=--help
 	@scripts/bench.sh publish $(OUT) --dir $(BUILD) --results $(BUILD)/benchmarks.json $(ARGS)
 
 # The second make sees the packages that the first one has installed.
