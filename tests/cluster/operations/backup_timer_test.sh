@@ -51,13 +51,13 @@ soon_exits "the status lists both backups" 0 '1 key.*2 keys' as_user 1 'sudo gur
 # ---- needrestart, set to restart services without asking, as on Ubuntu ----
 
 must as_root 1 'echo "\$nrconf{restart} = q(a);" >/etc/needrestart/conf.d/automatic.conf'
-before=$(main_pids)
+old_pids=$(main_pids)
 must install_package 1 "$PACKAGE"
 exits "needrestart finds the outdated services, and defers them" 0 'being deferred.*gureum-gate@n1-gate.service.*gureum@n1.service' as_root 1 'needrestart -l'
-equals "installing the package has restarted nothing" "$before" "$(main_pids)"
+equals "installing the package has restarted nothing" "$old_pids" "$(main_pids)"
 equals "and has left the timer running" 'enabled active' "$(timer)"
 must as_root 1 'rm /etc/needrestart/conf.d/gureum.conf && needrestart -l'
-lacks "without the exemption, needrestart restarts both services" -wF "${before// /$'\n'}" main_pids
+lacks "without the exemption, needrestart restarts both services" -wF "${old_pids// /$'\n'}" main_pids
 
 # ---- the end ----
 

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # What the tests of dynamo's grader share. Grading keeps one processor busy for minutes, so those tests are separate scripts.
-# shellcheck source-path=SCRIPTDIR source=../../lib.sh
+# shellcheck source=tests/cluster/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../../lib.sh"
 
 BUILD=$(realpath --relative-to="$TOP" "$KV_BIN/..")
