@@ -29,9 +29,10 @@ must kvbench --timeout "$DEADLINE_MS" --load --records $KEYS --value-size 500 --
 await 30 no_hints
 # The round that is under way may have passed a partition before the load reached it.
 soon "every node compares all it holds within a round" $((3 * INTERVAL)) rounds_are $(($(rounds) + 2))
-before=$(sum_of entropy_bytes_sent) from=$(sum_of entropy_rounds)
-compared=$(sum_of entropy_partitions_compared) sent=$(sum_of entropy_rows_sent)
-soon "rounds follow each other" $((4 * INTERVAL)) eval '[ $(($(sum_of entropy_rounds) - from)) -ge 10 ]'
+before=$(sum_of entropy_bytes_sent) compared=$(sum_of entropy_partitions_compared) sent=$(sum_of entropy_rows_sent)
+from=$(sum_of entropy_rounds)
+# Most of each node's first round may precede the counts above. Only with five rounds each is that at most a fifth of the work.
+soon "rounds follow each other" $((10 * INTERVAL)) eval '[ $(($(sum_of entropy_rounds) - from)) -ge 25 ]'
 took=$(($(sum_of entropy_rounds) - from)) # of five nodes
 bytes=$(($(sum_of entropy_bytes_sent) - before))
 compared=$(($(sum_of entropy_partitions_compared) - compared))
