@@ -300,7 +300,7 @@ class Comparison:
         for key, (_, kind) in zip(keys, pipeline(self.redis, [["TYPE", key] for key in keys])):
             name, *arguments = ["PFCOUNT"] if key.startswith(b"hll") else READ_ALL[kind]
             reads += [[name, key, *arguments], ["PEXPIRETIME", key]]
-            if key.startswith(b"group"):
+            if kind == b"stream":
                 reads.append(["XINFO", "STREAM", key, "FULL", "COUNT", "0"])
         for words, theirs, ours in zip(reads, pipeline(self.redis, reads), self.run_gate(run_plain, reads, None)):
             if not self.same(words, theirs, ours):

@@ -47,8 +47,8 @@ TEMPLATES = {
         XRANGE k r r [COUNT n]|XREVRANGE k r r [COUNT n]|XTRIM k MAXLEN [=] n [LIMIT n]|XTRIM k MINID d
         XREAD [COUNT n] STREAMS k d|XREAD [COUNT n] [BLOCK 1] STREAMS k k d d|XREAD STREAMS k k $ d
         XGROUP CREATE k p d [MKSTREAM]|XREADGROUP GROUP p q STREAMS k k > u|XACK k p {d}|XPENDING k p|XCLAIM k p q 0 d
-        XAUTOCLAIM k p q 0 r|XINFO CONSUMERS k p""",
-    # The gateway counts a stream's entries from its first group on, so only XGROUP creates these streams.
+        XAUTOCLAIM k p q 0 r|XINFO CONSUMERS k p|XINFO STREAM k""",
+    # Only XGROUP creates these streams, so that most commands find a group.
     "group": """
         XADD k NOMKSTREAM a {f v}|XADD k NOMKSTREAM j f v|XADD k NOMKSTREAM 3-* f v|XADD k NOMKSTREAM MAXLEN 7 3-* f v
         XDEL k j|XTRIM k MINID j|XLEN k|XREVRANGE k r r [COUNT n]|XREAD STREAMS k j|XGROUP CREATE k p 0 MKSTREAM

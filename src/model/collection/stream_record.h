@@ -8,8 +8,8 @@
  *     PENDING     group, ID                 delivery time, deliveries, consumer
  *     OWNED       group, consumer, ID       (an index of PENDING by consumer)
  *
- * Numbers have 8 bytes. A string has a length of 2 bytes unless it comes last. A stream has no records until XGROUP or XSETID
- * needs them. Its inline form then has the kind X. After root_salvage, any record may be missing. */
+ * Numbers have 8 bytes. A string has a length of 2 bytes unless it comes last. A stream has no records until XGROUP, XSETID or the
+ * removal of an entry needs them. Its inline form then has the kind X. After root_salvage, any record may be missing. */
 #ifndef COLLECTION_STREAM_RECORD_H
 #define COLLECTION_STREAM_RECORD_H
 

@@ -303,12 +303,17 @@ static void an_inline_stream_without_groups_can_reach_the_limit(void **state)
     assert_int_equal(try_run(&flat, line), KV_E_TOO_LARGE);
 }
 
+static bool reply_has(const struct subject *s, const char *text)
+{
+    return memmem(s->reply.data, s->reply.len, text, strlen(text));
+}
+
 static void expect_idle(const char *line, uint64_t after_ms, const char *idle)
 {
     store.now_ms += after_ms;
     run(&flat, line);
     run(&flat, "xinfo consumers k g");
-    assert_non_null(memmem(flat.reply.data, flat.reply.len, idle, strlen(idle)));
+    assert_true(reply_has(&flat, idle));
 }
 
 static void a_polling_consumer_is_not_idle(void **state)
@@ -320,6 +325,27 @@ static void a_polling_consumer_is_not_idle(void **state)
     expect_idle("xgroup createconsumer k g c", 1, "idle\r\n:10000\r");
     expect_idle("xreadgroup group g c streams k >", 0, "idle\r\n:0\r");
     expect_idle("xautoclaim k g c 0 0", 10000, "idle\r\n:0\r");
+}
+
+static void a_stream_without_groups_counts_its_removed_entries(void **state)
+{
+    static const struct {
+        const char *removal, *counters;
+    } CASES[] = {
+        {"xtrim k maxlen 1", "\r\n0-0\r\n$13\r\nentries-added\r\n:3000\r"},
+        {"xadd k maxlen 0 * f v", "\r\n0-0\r\n$13\r\nentries-added\r\n:3001\r"},
+        {"xdel k 7 5", "\r\n7-0\r\n$13\r\nentries-added\r\n:3000\r"},
+    };
+    for (size_t i = 0; i < sizeof CASES / sizeof *CASES; i++) {
+        begin(PAGE_MIN_BYTES);
+        fill(2999);
+        flush();
+        memset(store.presence, PAGE_REMOTE, store.count);
+        run(&paged, CASES[i].removal);
+        run(&paged, "xadd k * f v");
+        run(&paged, "xinfo stream k");
+        assert_true(reply_has(&paged, CASES[i].counters));
+    }
 }
 
 static void a_damaged_record_is_rejected(void **state)
@@ -343,6 +369,7 @@ int main(void)
         cmocka_unit_test(a_full_stream_can_be_drained),
         cmocka_unit_test(an_inline_stream_without_groups_can_reach_the_limit),
         cmocka_unit_test(a_polling_consumer_is_not_idle),
+        cmocka_unit_test(a_stream_without_groups_counts_its_removed_entries),
         cmocka_unit_test(a_damaged_record_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, tear_down);

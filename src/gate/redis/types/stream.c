@@ -96,6 +96,16 @@ static uint32_t round_down_to_nodes(struct items *stream, uint32_t entries, uint
     return whole;
 }
 
+/* The length is the number of added entries only until the first removal. */
+static void start_counting(struct items *stream)
+{
+    struct stream_record counters = {.kind = STREAM_COUNTERS};
+    if (stream_load(stream, &counters))
+        return;
+    counters.count = stream_length(stream);
+    stream_store(stream, &counters);
+}
+
 /* Returns the number of removed entries. */
 static uint32_t trim(struct items *stream, const struct change *c)
 {
@@ -108,6 +118,8 @@ static uint32_t trim(struct items *stream, const struct change *c)
     int64_t limit = c->limit < 0 ? DEFAULT_TRIM_LIMIT : c->limit;
     if (c->approximate)
         excess = round_down_to_nodes(stream, limit && limit < excess ? (uint32_t)limit : excess, length);
+    if (excess > 0)
+        start_counting(stream);
     items_delete(stream, STREAM_FIRST_ENTRY, excess);
     return excess;
 }
@@ -131,7 +143,7 @@ static void keep_room_for_groups(struct items *stream)
 {
     size_t limit_bytes = max_u64(stream->limit_bytes, COLLECTION_MAX_BYTES);
     size_t needed_bytes = stream->bytes + limit_bytes / GROUPS_SHARE;
-    /* An inline stream without groups may use the whole limit. */
+    /* An inline stream without records may use the whole limit. */
     if (needed_bytes > limit_bytes && (stream->root || stream_is_record(items_at(stream, stream->count - 1))))
         stream->bytes = needed_bytes;
 }
@@ -195,8 +207,7 @@ void type_xdel(struct type_call *t)
     for (uint32_t i = 2; t->value.there && i < t->count; i++)
         if (!stream_parse_id(t, t->words[i], &id))
             return;
-    struct stream_record counters = {.kind = STREAM_COUNTERS};
-    bool counts = stream_load(&t->items, &counters);
+    struct stream_record counters = stream_counters(&t->items);
     for (uint32_t i = 2; t->value.there && i < t->count && stream_parse_id(t, t->words[i], &id); i++) {
         if (!items_remove(&t->items, stream_id_encode(id, name)))
             continue;
@@ -205,7 +216,7 @@ void type_xdel(struct type_call *t)
             counters.id = id;
     }
     t->changed = removed > 0;
-    if (t->changed && counts)
+    if (t->changed)
         stream_store(&t->items, &counters);
     reply_integer(t->reply, removed);
 }
