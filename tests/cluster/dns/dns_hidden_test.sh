@@ -99,14 +99,26 @@ exits "an import keeps such records, and warns" 0 \
 
 must kvcli dns add h.s.lab A 192.0.2.1
 must kvcli dns add s.lab TXT old
-exits "a new zone warns about its parent's records" 0 'hides 2 records of the zone lab, beginning at s.lab' kvcli dns zone add s.lab
+must kvcli dns add cut.s.lab NS a.lab
+exits "a new zone warns about its parent's records" 0 'hides 3 records of the zone lab, beginning at s.lab' kvcli dns zone add s.lab
 exits "show finds such a record" 0 '192.0.2.1 ; not served, because s.lab is a separate zone' kvcli dns show h.s.lab
-check "del removes it" kvcli dns del h.s.lab
+shadowed() { kvcli dns "$1" lab | sed -n 's/\t.* ; not served, because \(.*\) is a separate zone.*/ \1/p' | tr '\n' '|'; }
+for verb in show export; do
+    equals "$verb of the parent marks them all" "s.lab. s.lab|cut.s.lab. s.lab|h.s.lab. s.lab|" "$(shadowed $verb)"
+done
+exits "also in JSON" 0 '"h.s.lab[^}]*"served": *false' kvcli --json dns export lab
+kvcli dns export lab >"$TMP/zone"
+exits "and an import keeps them" 0 ' 0 of them new, 0 removed' kvcli dns import "$TMP/zone"
+check "del removes a delegation inside the child" kvcli dns del cut.s.lab
+check "and any other record" kvcli dns del h.s.lab
 exits "so that it is gone" 1 'no such name' kvcli dns show h.s.lab
 check "also at the child's apex" kvcli dns del s.lab TXT
 printf '@ 60 SOA a.lab. b 1 1 1 1 1\n@ NS a.lab.\n' >"$TMP/child"
 exits "an import warns too, but not about the delegation" 0 'hides 1 record of' kvcli dns import "$TMP/child" far.lab
+equals "the export marks neither the delegation nor its glue" "far.lab. far.lab|" "$(shadowed export)"
 exits "del leaves the parent's glue alone" 1 'no such record' kvcli dns del ns.far.lab
+must kvcli dns zone del far.lab
+equals "a deleted zone hides nothing" "" "$(shadowed export)"
 
 # ---- name servers that do not resolve ----
 

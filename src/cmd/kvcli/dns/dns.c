@@ -148,8 +148,8 @@ static int show_name(struct dns_work *w, struct bytes name)
     for (; exit == EXIT_OK && w->zone; exit = dns_work_find_parent(w)) {
         const struct dns_node *n = dns_zone_find(w->zone, name);
         for (uint32_t i = 0; n && i < n->count; i++)
-            if (w->zone == own || dns_is_shadowed(w->zone, n, n->records[i]))
-                return dns_print(w, n, w->zone == own ? NULL : own);
+            if (w->zone == own || dns_is_shadowed(own, n, n->records[i]))
+                return dns_print(w, n);
     }
     return exit == EXIT_OK ? dns_work_not_found(w, "name") : exit;
 }
@@ -164,7 +164,7 @@ static int show(struct dns_work *w)
     if (exit != EXIT_OK)
         return exit;
     if (bytes_eq(bytes_of(name, len), dns_node_name(w->zone->apex)))
-        return dns_print(w, NULL, NULL);
+        return dns_print(w, NULL);
     return show_name(w, bytes_of(name, len));
 }
 

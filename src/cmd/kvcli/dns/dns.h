@@ -119,7 +119,7 @@ int dns_import(struct dns_work *w);
 /* dns_file.c */
 int dns_export(struct dns_work *w);
 
-/* All served records below `top` (the zone, or one name), sorted. `child` is a zone that shadows the name, or NULL. */
-int dns_print(struct dns_work *w, const struct dns_node *only, const struct dns_zone *child);
+/* Prints the records of w->zone, or of `only` if it is not NULL, sorted. */
+int dns_print(struct dns_work *w, const struct dns_node *only);
 
 #endif

@@ -290,14 +290,13 @@ static const char *apex_removal_problem(const struct dns_work *w, const struct d
                : NULL;
 }
 
-enum del_scope { ANY_RECORD, SHADOWED_RECORD };
-
-static int remove_matches(struct dns_work *w, const struct dns_part_record *pattern, enum del_scope scope)
+/* `own` is the zone that contains the name. A zone above it loses only the records that `own` shadows. */
+static int remove_matches(struct dns_work *w, const struct dns_part_record *pattern,
+                          const struct dns_zone *own)
 {
     const struct dns_node *n = dns_zone_find(w->zone, pattern->owner);
     for (uint32_t i = 0; n && i < n->count; i++)
-        if (matches(n->records[i], pattern) &&
-            (scope == ANY_RECORD || dns_is_shadowed(w->zone, n, n->records[i])) &&
+        if (matches(n->records[i], pattern) && (w->zone == own || dns_is_shadowed(own, n, n->records[i])) &&
             dns_work_remove(w, n, n->records[i]))
             return dns_work_no_memory(w);
     return EXIT_OK;
@@ -314,11 +313,12 @@ int dns_edit_del(struct dns_work *w)
     const char *problem = is_apex(w, pattern.owner) ? apex_removal_problem(w, &pattern) : NULL;
     if (problem)
         return refuse_conflict(w, problem);
-    exit = remove_matches(w, &pattern, ANY_RECORD);
+    const struct dns_zone *own = w->zone;
+    exit = remove_matches(w, &pattern, own);
     while (exit == EXIT_OK && w->zone && w->draft.removed_count == 0) {
         exit = dns_work_find_parent(w);
         if (exit == EXIT_OK && w->zone)
-            exit = remove_matches(w, &pattern, SHADOWED_RECORD);
+            exit = remove_matches(w, &pattern, own);
     }
     if (exit != EXIT_OK)
         return exit;

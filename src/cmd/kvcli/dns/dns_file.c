@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/kvcli/dns/dns.h"
+#include "cmd/kvcli/dns/dns_shadow.h"
 #include "dns/zonefile/contents.h"
 #include "app/output.h"
 
@@ -29,8 +29,7 @@ enum ttl_view { SERVED_TTL, TTL_WITHOUT_LEASES };
 struct printer {
     struct dns_work *work;
     enum ttl_view view;
-    const struct dns_zone *child; /* The zone that shadows the printed name, or NULL. */
-    uint32_t permanent_ttl;       /* the lowest among the permanent records of the current set */
+    uint32_t permanent_ttl; /* the lowest among the permanent records of the current set */
     struct buf line;
 };
 
@@ -60,14 +59,16 @@ static void explain_unreachable(const struct printer *p, const struct dns_node *
                                 char reason[REASON_MAX])
 {
     char name[DNS_NAME_TEXT_MAX];
+    const struct dns_zone *nearest = dns_zones_find(&p->work->zones, dns_node_name(n));
+    bool shadowed = nearest != p->work->zone && dns_is_shadowed(nearest, n, r);
     const struct dns_node *cause =
-        p->child ? p->child->apex : dns_zone_occluder(p->work->zone, dns_node_name(n), r->type);
+        shadowed ? nearest->apex : dns_zone_occluder(p->work->zone, dns_node_name(n), r->type);
     reason[0] = 0;
     if (!cause || r->hidden)
         return;
     dns_name_print(dns_node_name(cause), name);
     (void)snprintf(reason, REASON_MAX, "%s %s", name,
-                   p->child ? "is a separate zone, and the record is in its parent"
+                   shadowed ? "is a separate zone, and the record is in its parent"
                             : dns_occlusion_text(!cause->cut));
 }
 
@@ -158,11 +159,13 @@ static int print_node(struct printer *p, const struct dns_node *n)
     return rc;
 }
 
-static int print_zone(struct dns_work *w, const struct dns_node *only, const struct dns_zone *child,
-                      enum ttl_view view)
+static int print_zone(struct dns_work *w, const struct dns_node *only, enum ttl_view view)
 {
+    int exit = only ? EXIT_OK : dns_work_read_children(w);
+    if (exit != EXIT_OK)
+        return exit;
     struct names names = {calloc(w->zone->node_count, sizeof(struct dns_node *)), 0};
-    struct printer printer = {.work = w, .view = view, .child = child};
+    struct printer printer = {.work = w, .view = view};
     int rc = names.list ? KV_OK : KV_E_NO_MEMORY;
     if (only)
         rc = print_node(&printer, only);
@@ -177,9 +180,9 @@ static int print_zone(struct dns_work *w, const struct dns_node *only, const str
     return rc ? cli_fail_status(w->cli, rc, kv_error_text(rc)) : EXIT_OK;
 }
 
-int dns_print(struct dns_work *w, const struct dns_node *only, const struct dns_zone *child)
+int dns_print(struct dns_work *w, const struct dns_node *only)
 {
-    return print_zone(w, only, child, SERVED_TTL);
+    return print_zone(w, only, SERVED_TTL);
 }
 
 int dns_export(struct dns_work *w)
@@ -191,6 +194,5 @@ int dns_export(struct dns_work *w)
     int exit = dns_work_open(w, bytes_of(name, len));
     if (exit != EXIT_OK)
         return exit;
-    return dns_zone_soa(w->zone) ? print_zone(w, NULL, NULL, TTL_WITHOUT_LEASES)
-                                 : dns_work_not_found(w, "zone");
+    return dns_zone_soa(w->zone) ? print_zone(w, NULL, TTL_WITHOUT_LEASES) : dns_work_not_found(w, "zone");
 }

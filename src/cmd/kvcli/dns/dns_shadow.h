@@ -5,9 +5,12 @@
 
 #include "cmd/kvcli/dns/dns.h"
 
-/* Whether a child zone that contains `n` shadows this record of its parent. The delegation and its glue are not shadowed:
- * they belong in the parent. */
-bool dns_is_shadowed(const struct dns_zone *parent, const struct dns_node *n, const struct dns_record *r);
+/* Whether the child zone, which contains `n`, shadows this record of its parent. The child's delegation and its glue are not
+ * shadowed: they belong in the parent. */
+bool dns_is_shadowed(const struct dns_zone *child, const struct dns_node *n, const struct dns_record *r);
+
+/* Reads into w->zones the child zones that may shadow a record of w->zone. */
+int dns_work_read_children(struct dns_work *w);
 
 /* Reads the nearest zone above w->zone into w->zone, which is NULL if there is none. */
 int dns_work_find_parent(struct dns_work *w);
