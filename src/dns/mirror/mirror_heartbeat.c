@@ -230,18 +230,21 @@ void dns_heartbeats_attend(struct dns_track *t)
 
 /* ---- records that are not served ---- */
 
-static bool is_served(const struct dns_zone *z, const struct dns_part_record *r)
+static bool is_served(const struct dns_track *t, const struct dns_part_record *r)
 {
-    return dns_node_find(dns_zone_find(z, r->owner), r->type, r->data) &&
+    const struct dns_zone *z = t->zone, *nearest = dns_zones_find(t->mirror->zones, r->owner);
+    /* During a reload, the served zones are other objects than those of the tracks. */
+    bool in_child_zone = nearest && nearest->apex->len > z->apex->len;
+    return !in_child_zone && dns_node_find(dns_zone_find(z, r->owner), r->type, r->data) &&
            !dns_zone_occluder(z, r->owner, r->type);
 }
 
 /* A heartbeat does not read its zone, and so cannot see that a concurrent change has hidden its record. Without its key, the
- * next heartbeat reads the zone, and fails or warns. */
+ * next heartbeat reads the zone, and fails, warns or stores the record in a child zone. */
 void dns_lease_expose_if_unserved(struct dns_entry *lease)
 {
     struct dns_part_record r = record_of(&lease->part);
-    if (is_served(lease->track->zone, &r)) {
+    if (is_served(lease->track, &r)) {
         lease->exposed_ms = 0;
     } else if (lease->exposed_ms <= lease->since_ms) {
         lease->exposed_ms = lease->track->mirror->now_ms + 1;

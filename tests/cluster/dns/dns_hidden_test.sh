@@ -113,6 +113,12 @@ check "del removes a delegation inside the child" kvcli dns del cut.s.lab
 check "and any other record" kvcli dns del h.s.lab
 exits "so that it is gone" 1 'no such name' kvcli dns show h.s.lab
 check "also at the child's apex" kvcli dns del s.lab TXT
+{ kvcli dns export lab && echo 'l.s.lab. 5 A 192.0.2.7 ; gureum: expires=3600'; } >"$TMP/zone"
+must kvcli dns import "$TMP/zone"
+within 20 eval '[ "$(kvcli scan dns//.will.lab | wc -l)" = 4 ]' || die "the server stores the will"
+soon "a heartbeat moves an imported lease into the child" 10 eval 'beat l.s.lab && kvcli dns export s.lab | grep "^l.s.lab"'
+must kvcli dns del l.s.lab
+check "del reaches the parent once the child has no match" kvcli dns del l.s.lab
 printf '@ 60 SOA a.lab. b 1 1 1 1 1\n@ NS a.lab.\n' >"$TMP/child"
 exits "an import warns too, but not about the delegation" 0 'hides 1 record of' kvcli dns import "$TMP/child" far.lab
 equals "the export marks neither the delegation nor its glue" "far.lab. far.lab|" "$(shadowed export)"

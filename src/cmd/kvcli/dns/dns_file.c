@@ -68,7 +68,7 @@ static void explain_unreachable(const struct printer *p, const struct dns_node *
         return;
     dns_name_print(dns_node_name(cause), name);
     (void)snprintf(reason, REASON_MAX, "%s %s", name,
-                   shadowed ? "is a separate zone, and the record is in its parent"
+                   shadowed ? "is a separate zone, and the record is in a zone above it"
                             : dns_occlusion_text(!cause->cut));
 }
 

@@ -99,7 +99,7 @@ static void print_warning(const struct shadow *s)
     fprintf(
         stderr,
         "kvcli: warning: the new zone hides %u %s of the zone %s, beginning at %s; kvcli dns del removes a "
-        "hidden record, and kvcli dns add creates it in the new zone\n",
+        "hidden record, and kvcli dns add then creates it in the new zone\n",
         s->count, human_word(s->count, "record", "records"), parent, first);
 }
 
