@@ -78,8 +78,8 @@ typedef void (*kv_lock_fn)(struct kv_lock *lock, const struct kv_lock_event *eve
 KV_CALL(int kv_lock(struct kv *kv, const void *name, size_t name_len, const struct kv_lock_options *options,
                     kv_lock_fn told, void *arg, struct kv_lock **out);)
 
-/* Lets the lock's key expire `after_ms` after its release, or after its hold if that ends later. Call it before kv_unlock. By default,
- * and with 0, the key stays. Returns KV_OK, or KV_E_INVALID unless `after_ms` is 0 or from KV_LOCK_TTL_MIN_MS to KV_LOCK_TIME_MAX_MS. */
+/* Lets the lock's key expire `after_ms` after its release, or a second more after its hold if that ends later. Call it before kv_unlock.
+ * By default, and with 0, the key stays. Returns KV_OK, or KV_E_INVALID unless `after_ms` is 0 or from KV_LOCK_TTL_MIN_MS to KV_LOCK_TIME_MAX_MS. */
 int kv_lock_expire(struct kv_lock *lock, uint64_t after_ms);
 
 /* Releases the lock, or stops waiting for it. The next event is the last. It is KV_LOCK_LOST if the lock turns out to have been lost

@@ -358,10 +358,11 @@ static enum contender_action begin_attempt(struct contender *c, uint64_t now_us,
     return CONTENDER_SEND;
 }
 
-/* Rule 5. Returns the TTL of the key. The nodes' time has reached at least that of the version which the release replaces. */
+/* Rule 5. Returns the TTL of the key. The nodes' time has reached at least that of the version which the release replaces.
+ * A waiter may believe in a hold for the margin longer, and a newcomer that finds no key does not queue. */
 static uint64_t key_ttl_ms(const struct contender *c)
 {
-    uint64_t kept_ms = c->own.lease_ms,
+    uint64_t kept_ms = c->own.lease_ms ? c->own.lease_ms + VERSION_MARGIN_US / MS : 0,
              ahead_ms = c->base.hlc ? minus(c->own.token, hlc_to_ms(c->base.hlc)) : 0;
     MUTANT(lock_expires_in_hold, kept_ms = 0);
     MUTANT(lock_expires_before_token, ahead_ms = 0);

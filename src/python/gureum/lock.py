@@ -275,7 +275,8 @@ class AsyncLock:
         key, key_ttl = to_bytes(self.name, "key"), None
         ahead_s = (self.token - time_ms(self._version)) / 1000 if self._version else 0
         if not held and self._expires and ahead_s <= TIME_MAX_S:
-            key_ttl = max(lease_s, ahead_s) + self._expires
+            # A waiter may believe in a hold for the margin longer, and a newcomer that finds no key does not queue.
+            key_ttl = max(lease_s + CLOCK_MARGIN_S if lease_s > 0 else 0, ahead_s) + self._expires
         write = Transaction(writes={key: value}, if_versions={key: self._version}, ttls={key: key_ttl})
         response = await write.send(self._gateways, self._via, self._ttl / 3, advice="")
         self._version, self._value = response.json["stamps"][0], value

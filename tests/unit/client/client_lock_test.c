@@ -334,13 +334,27 @@ static void a_released_lock_expires_after_its_hold_and_its_token(void **state)
     assert_int_equal(key.ttl_ms, 0);
     now_us += SECOND;
     release(&a);
-    assert_int_equal(key.ttl_ms, 4000 + 2000);
+    assert_int_equal(key.ttl_ms, 4000 + 1000 + 2000);
     clock_error_ms = 60000;
     acquire(&a, AT_ONCE);
     a.expire_ms = 2000;
     assert_int_equal(key.ttl_ms, 0);
     release(&a);
     assert_int_equal(key.ttl_ms, 60000 + 2000);
+}
+
+static void a_waiter_has_its_turn_after_a_hold_before_the_key_expires(void **state)
+{
+    struct contender a, b;
+    begin(&a, (struct kv_lock_options){.hold_ms = 5000});
+    a.expire_ms = KV_LOCK_TTL_MIN_MS;
+    assert_int_equal(serve(&a), KV_LOCK_ACQUIRED);
+    release(&a);
+    uint64_t expires_us = now_us + key.ttl_ms * 1000;
+    now_us += 3 * SECOND;
+    begin(&b, DEFAULTS);
+    assert_int_equal(serve(&b), KV_LOCK_WAITING);
+    assert_true(b.view.free_us + SECOND / 2 < expires_us);
 }
 
 static void a_creator_that_was_paused_takes_a_fresh_token(void **state)
@@ -605,6 +619,7 @@ int main(void)
         TEST(a_wrong_clock_ousts_no_holder),
         TEST(a_lease_without_a_ttl_ends_by_its_timestamp),
         TEST(a_released_lock_expires_after_its_hold_and_its_token),
+        TEST(a_waiter_has_its_turn_after_a_hold_before_the_key_expires),
         TEST(a_creator_that_was_paused_takes_a_fresh_token),
         TEST(waiters_take_turns_and_only_the_next_watches_the_lock),
         TEST(a_lock_without_rivals_leaves_no_other_key),
