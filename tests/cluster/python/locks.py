@@ -131,7 +131,11 @@ def dead_holders():
 
 
 def expiry():
+    began = time.monotonic()
     db.lock("order/1", hold=LONG_TTL, expires=1).release()
+    released = db.get("order/1", strict=True)
+    equals("a released lock outlasts its hold by the waiters' margin and its expiry", True,
+           released.ttl + time.monotonic() - began > LONG_TTL + 1.7)
     kvcli("lock", "--hold", str(LONG_TTL), "--expires", "1", "order/2", "--", "true")
     equals("a released lock does not expire in its hold", [True, True],
            [LONG_TTL / 2 < db.get(name, strict=True).ttl < 2 * LONG_TTL for name in ("order/1", "order/2")])
